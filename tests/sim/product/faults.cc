@@ -265,19 +265,19 @@ void cause_faults(Scenario& s, const std::vector<Fault>& faults) {
 
 }  // namespace
 
+void set_memory_alarm(BrokerCluster& cluster, std::uint32_t number, bool on) {
+  if (!cluster.serves(number)) return;
+  BrokerNode& node = *cluster.node(number);
+  broker::BrokerShard& shard = node.shard(0);
+  node.run_on_shard(
+      0, [&] { shard.memory_monitor()->set_limit(on ? 1 : shard.config().memory_high_watermark); });
+}
+
 // An alarm blocks publishers and excuses nothing, so no node counts as disturbed.
 void raise_memory_alarm(Scenario& s, std::uint32_t number) {
-  const auto set_alarm = [&s, number](bool on) {
-    if (!s.cluster.serves(number)) return;
-    BrokerNode& node = *s.cluster.node(number);
-    broker::BrokerShard& shard = node.shard(0);
-    node.run_on_shard(0, [&] {
-      shard.memory_monitor()->set_limit(on ? 1 : shard.config().memory_high_watermark);
-    });
-  };
-  set_alarm(true);
+  set_memory_alarm(s.cluster, number, true);
   s.pause(1, 6000);
-  set_alarm(false);
+  set_memory_alarm(s.cluster, number, false);
 }
 
 void transfer_queue(Scenario& s, const cluster::metadata::QueueRecord& queue) {

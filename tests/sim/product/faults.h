@@ -8,6 +8,8 @@
 
 namespace ringtail::sim::product {
 
+// Does nothing if the node does not serve.
+void set_memory_alarm(BrokerCluster& cluster, std::uint32_t number, bool on);
 // Returns when the alarm has ended.
 void raise_memory_alarm(Scenario& scenario, std::uint32_t number);
 // Asks for a planned handover to a random replica, if the queue has a master and replicas.

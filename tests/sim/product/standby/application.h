@@ -52,7 +52,7 @@ class Application {
   virtual void start() = 0;
   // Adds the next branch.
   virtual void fork(const Promotion& promotion) = 0;
-  // Reads all that a healthy site without traffic has, and removes nothing.
+  // Reads all that a healthy site without traffic has, and removes nothing that it need not.
   virtual void verify(Site& site) = 0;
   // Its queues whose messages stay while there is no traffic.
   virtual std::vector<std::string> steady_queues() const { return {}; }
@@ -83,6 +83,8 @@ enum class QueueKind : std::uint8_t {
   kUnconsumed,
   kPriorities,
   kRetried,
+  kGrouped,
+  kLimited,
   kPurged,
   kRedeclared,
   kDeduplicated,

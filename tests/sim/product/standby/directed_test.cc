@@ -162,6 +162,25 @@ TEST_CASE("a switch goes on for as long as its drain copies messages, and no lon
   });
 }
 
+TEST_CASE("a standby drops what the primary's length limit has dropped, and nothing else") {
+  constexpr int kLimit = 10;
+  const auto prepare = [](Session& session) {
+    declare_bound_queue(session, "q", amqp::FieldTable().set("x-max-length", kLimit));
+  };
+  run_paired(kSingleNodes, prepare, [&](Session& session) {
+    Sites& s = session.s;
+    session.client->subscribe("q", 1);
+    for (int number = 0; number < 10 * kLimit; ++number) {
+      CHECK(session.client->publish(kDirectExchange, "q", std::to_string(number), {}));
+    }
+    s.await("a complete copy", [&, since = s.now()] {
+      return s.complete_time(s.standby(), *s.role(s.standby())) > since;
+    });
+    // The limit does not count the message that the consumer holds.
+    CHECK(s.stats(s.standby(), "q").value().messages_ready == kLimit + 1);
+  });
+}
+
 TEST_CASE("a stream that is promoted while it catches up knows the ids of its messages") {
   constexpr std::uint64_t kMessages = 100;
   const auto prepare = [](Session& session) {

@@ -5,6 +5,7 @@
 #include <deque>
 #include <utility>
 
+#include "tests/sim/product/queue_features.h"
 #include "tests/sim/product/standby/application.h"
 
 namespace ringtail::sim::product::paired {
@@ -28,6 +29,14 @@ class QueueApplication final : public Application {
     if (kind == QueueKind::kRetried) {
       arguments_.set("x-delayed-retry-type", "all");
       arguments_.set("x-delayed-retry-min", 200).set("x-delayed-retry-max", kRetryMax);
+    }
+    if (kind == QueueKind::kGrouped) {
+      arguments_.set("x-message-group-header", kGroupHeader);
+      arguments_.set("x-message-group-look-ahead", static_cast<std::int64_t>(s_.between(1, 30)));
+    }
+    if (kind == QueueKind::kLimited) {
+      arguments_.set("x-overflow", "reject-publish");
+      arguments_.set("x-max-length", static_cast<std::int64_t>(s_.between(3, 30)));
     }
     if (kind == QueueKind::kDeduplicated) {
       arguments_.set("x-message-deduplication", true).set("x-cache-ttl", 3'600'000);
@@ -76,7 +85,7 @@ class QueueApplication final : public Application {
       });
     }
     await_no_consumers(site, name_);
-    if (kind_ == QueueKind::kRetried) s_.fibers.pass(kRetryMax + kDelayTolerance);
+    if (kind_ == QueueKind::kRetried) s_.fibers.pass(kRetryMax + delay_tolerance());
     const std::uint64_t count = s_.stats(site, name_)->messages_ready;
     session.client->subscribe(name_, 0);
     std::vector<std::size_t> present;
@@ -84,6 +93,8 @@ class QueueApplication final : public Application {
       const std::optional<std::string> body = session.client->receive(kCalmLimit);
       if (!body) throw Stuck{fmt::format("{} delivers {} of {} messages", name_, at, count)};
       present.push_back(take(session, *body));
+      // Only that releases the next message of the group.
+      if (kind_ == QueueKind::kGrouped) session.client->settle(Settlement::kAcknowledge);
     }
     session.client.reset();
     check_order(session, present);
@@ -99,7 +110,7 @@ class QueueApplication final : public Application {
     Ms confirmed = kNever;
     Ms delay = 0;
     std::size_t padding = 0;
-    std::uint8_t priority = 0;
+    std::uint8_t lane = 0;  // its priority or group; order is kept within each
     bool is_persistent = true;
   };
   // Of one message in one branch.
@@ -121,6 +132,8 @@ class QueueApplication final : public Application {
 
   bool is_wiped() const { return kind_ == QueueKind::kPurged || kind_ == QueueKind::kRedeclared; }
 
+  Ms delay_tolerance() const { return kDelayTolerance + s_.clock_steps; }
+
   Fate& fate_of(const Session& session, std::size_t id) {
     std::deque<Fate>& fates = branches_.at(session.branch).fates;
     if (id >= fates.size()) fates.resize(id + 1);
@@ -134,8 +147,11 @@ class QueueApplication final : public Application {
   bool send(Session& session, std::size_t id, const std::string& body) {
     const Sent& message = sent_[id];
     amqp::BasicProperties properties;
-    properties.priority = message.priority;
-    if (kind_ == QueueKind::kDeduplicated) {
+    if (kind_ == QueueKind::kPriorities) {
+      properties.priority = message.lane;
+    } else if (kind_ == QueueKind::kGrouped) {
+      properties.headers = amqp::FieldTable().set(kGroupHeader, std::to_string(message.lane));
+    } else if (kind_ == QueueKind::kDeduplicated) {
       properties.headers = amqp::FieldTable().set("x-deduplication-header", std::to_string(id));
     } else if (message.delay != 0) {
       properties.headers =
@@ -153,14 +169,17 @@ class QueueApplication final : public Application {
     message.padding = s_.chance(0.03) ? s_.between(4000, 20'000) : s_.between(0, 200);
     message.is_persistent = kind_ == QueueKind::kDeduplicated || s_.chance(0.95);
     if (kind_ == QueueKind::kDelayed) message.delay = s_.between(1, 2500);
-    if (kind_ == QueueKind::kPriorities)
-      message.priority = static_cast<std::uint8_t>(s_.between(0, 3));
+    if (kind_ == QueueKind::kPriorities || kind_ == QueueKind::kGrouped)
+      message.lane = static_cast<std::uint8_t>(s_.between(0, 3));
     Fate& fate = fate_of(session, id);
     fate.belongs = true;
     // A node without a lease may still route to the queue that was deleted.
     fate.may_be_gone = !message.is_persistent || branches_[session.branch].wipes != 0 ||
                        (is_wiped() && !s_.cluster.knows_all(session.node));
-    if (!send(session, id, body_of(id))) return false;
+    if (!send(session, id, body_of(id))) {
+      if (kind_ == QueueKind::kLimited) s_.note("refused by a length limit");
+      return false;
+    }
     fate.confirmed = message.confirmed = s_.now();
     s_.note("confirmed", fmt::format("{} #{} at node {}", name_, id, session.node));
     if (s_.feed_budget != 0 && message.padding > s_.feed_budget) s_.note("feed overflowed");
@@ -250,7 +269,7 @@ class QueueApplication final : public Application {
     };
     if (!fate.belongs) fail("was sent to the other site after a forced promotion");
     if (fate.gone < session.began) fail(fmt::format("is back; it was gone at {} ms", fate.gone));
-    if (s_.now() + kDelayTolerance < sent_[id].sent + sent_[id].delay) fail("has come early");
+    if (s_.now() + delay_tolerance() < sent_[id].sent + sent_[id].delay) fail("has come early");
     const std::size_t here = &session.site == s_.sites.data() ? 0 : 1;
     if (fate.delivered.at(1 - here) < session.began && kind_ != QueueKind::kDelayed &&
         !resent_.contains(id)) {
@@ -263,13 +282,13 @@ class QueueApplication final : public Application {
 
   void check_order(const Session& session, const std::vector<std::size_t>& present) {
     if (kind_ == QueueKind::kDelayed) return;
-    std::map<std::uint8_t, std::size_t> latest;  // by priority
+    std::map<std::uint8_t, std::size_t> latest;  // by lane
     std::set<std::size_t> seen;
     for (const std::size_t id : present) {
       if (!seen.insert(id).second && !fate_of(session, id).may_lack_key)
         s_.fail(fmt::format("{} has #{} twice", name_, id));
       if (resent_.contains(id) || kind_ == QueueKind::kRetried) continue;
-      std::size_t& ahead = latest.try_emplace(sent_[id].priority, id).first->second;
+      std::size_t& ahead = latest.try_emplace(sent_[id].lane, id).first->second;
       if (sent_[id].confirmed < sent_[ahead].sent) {
         s_.fail(fmt::format("{}: #{} has overtaken #{}", name_, ahead, id));
       }
@@ -284,7 +303,7 @@ class QueueApplication final : public Application {
       if (present.contains(id)) {
         s_.note("message found", fmt::format("{} #{}", name_, id));
         fate.confirmed = std::min(fate.confirmed, s_.now());
-        fate.may_be_gone = !sent_[id].is_persistent;
+        fate.may_be_gone = !sent_[id].is_persistent || kind_ == QueueKind::kGrouped;
       } else if (fate.is_required()) {
         s_.fail(fmt::format("{} #{} is missing at {}; it was confirmed at {} ms", name_, id,
                             session.site.name, fate.confirmed));

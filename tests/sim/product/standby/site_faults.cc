@@ -1,9 +1,12 @@
 // The faults of both sites and of the link. Each function begins one, lets it last, and ends it.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <memory>
 
 #include "cluster/metadata/views/queue_view.h"
+#include "tests/sim/product/faults.h"
+#include "tests/sim/product/resources.h"
 #include "tests/sim/product/standby/sites.h"
 
 namespace ringtail::sim::product::paired {
@@ -92,6 +95,36 @@ void slow_down_disk(Sites& s, Site& /*site*/, std::uint32_t node) {
   disk.sync_max_ns = runtime::SimDiskOptions().sync_max_ns;
 }
 
+void stop_disk(Sites& s, Site& /*site*/, std::uint32_t node) {
+  s.cluster.host(node).drive().set_hanging(true);
+  let_it_last(s);
+  s.cluster.host(node).drive().set_hanging(false);
+}
+
+// Writes fail at once, or the disk alarm comes first.
+void exhaust_disk(Sites& s, Site& /*site*/, std::uint32_t node) {
+  runtime::SimDrive& drive = s.cluster.host(node).drive();
+  drive.options().capacity_bytes =
+      drive.used_bytes() + (s.chance(0.6) ? 0 : s.between(0, kDiskFreeLimit));
+  let_it_last(s);
+  drive.options().capacity_bytes = runtime::SimDiskOptions().capacity_bytes;
+}
+
+void exhaust_memory(Sites& s, Site& /*site*/, std::uint32_t node) {
+  set_memory_alarm(s.cluster, node, true);
+  let_it_last(s);
+  set_memory_alarm(s.cluster, node, false);
+}
+
+void step_wall_clock(Sites& s, Site& site, std::uint32_t node) {
+  const Ms step = s.between(1, s.chance(0.5) ? 1000 : 15'000);
+  runtime::SimHost& host = s.cluster.host(node);
+  host.set_wall_skew_ms(host.wall_skew_ms() +
+                        static_cast<std::int64_t>(step) * (s.chance(0.5) ? 1 : -1));
+  site.highest_skew_ms = std::max(site.highest_skew_ms, host.wall_skew_ms());
+  s.clock_steps += step;
+}
+
 void cut_link(Sites& s, Site& /*site*/, std::uint32_t /*node*/) {
   s.set_link_cut(true);
   let_it_last(s);
@@ -120,6 +153,10 @@ constexpr SiteFault kSiteFaults[] = {
     {"partial partition", cut_one_path},
     {"handovers", hand_over_masters},
     {"slow disk", slow_down_disk},
+    {"hung disk", stop_disk},
+    {"full disk", exhaust_disk},
+    {"memory alarm", exhaust_memory},
+    {"clock step", step_wall_clock},
     {"link cut", cut_link},
     {"link delay", delay_link},
 };

@@ -11,6 +11,7 @@
 #include "broker/runtime/sim/sim_env.h"
 #include "cluster/metadata/views/queue_view.h"
 #include "queue/registry/queue_registry.h"
+#include "tests/sim/product/resources.h"
 #include "tests/sim/seeds.h"
 
 namespace ringtail::sim::product::paired {
@@ -42,7 +43,7 @@ Sites::Sites(std::uint64_t seed)
   cluster.world.set_buggify(chance(0.3));
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
   cluster.sizes.stream_checkpoint_bytes = between(200, 3000);
-  if (chance(0.5)) cluster.memory_budget = 4096;
+  if (chance(0.5)) cluster.memory_budget = chance(0.3) ? 0 : 4096;
   pages_everything_ = chance(0.15);
   if (chance(0.5)) feed_budget = between(2000, 16'000);
   cluster.configure = std::bind_front(&Sites::configure, this);
@@ -51,9 +52,10 @@ Sites::Sites(std::uint64_t seed)
       if (cluster.node(number) == &node) management.node_started(number);
     }
   };
-  for (const Site& site : sites) {
+  for (Site& site : sites) {
     const auto skew = static_cast<std::int64_t>(between(0, 2 * kSkewMs)) - kSkewMs;
     if (chance(0.5)) continue;
+    site.highest_skew_ms = skew;
     for (const std::uint32_t node : site.nodes) cluster.host(node).set_wall_skew_ms(skew);
   }
   link_delay_ = chance(0.3) ? 0 : between(1, 40);
@@ -78,6 +80,7 @@ void Sites::configure(std::uint32_t node, runtime::Config& config) {
     config.cluster.peers.push_back(BrokerCluster::name_of(peer));
   }
   config.services[5].listeners = {{"", kStreamPort}};
+  config.disk_free_limit = kDiskFreeLimit;
   if (pages_everything_) config.paging_ratio = 1e-15;
 }
 
@@ -108,14 +111,16 @@ void Sites::supervise(const Site& site, std::uint32_t number) {
   BrokerNode* const node = cluster.node(number);
   if (node == nullptr || cluster.frozen(number) || cluster.stopping(number)) return;
   if (const runtime::Status why = node->lost().ok() ? node->failed() : node->lost(); !why.ok()) {
-    if (why.code() != runtime::Code::kUnavailable) fail("a node has ended: " + why.text());
+    if (why.code() != runtime::Code::kUnavailable && why.code() != runtime::Code::kNoSpace)
+      fail("a node has ended: " + why.text());
     note("node restarts itself", fmt::format("node {}: {}", number, why.text()));
     cluster.kill(number);
     return revive(site, number);
   }
   for (std::size_t shard = 0; feed_budget != 0 && shard < node->shards(); ++shard) {
     runtime::MemoryPool& feeds = node->shard(shard).stores().memory().pools().feeds;
-    if (feeds.used() > feeds.limit() && violations.empty()) {
+    // A lowered watermark lowers the limit below what the feeds may already hold.
+    if (feeds.limit() == feed_budget && feeds.used() > feed_budget && violations.empty()) {
       fail(fmt::format("promise 2: the feeds of node {} hold {} bytes, and may hold {}", number,
                        feeds.used(), feeds.limit()));
     }
@@ -258,8 +263,8 @@ std::optional<queue::QueueStats> Sites::stats(const Site& site, const std::strin
 
 Ms Sites::complete_time(const Site& standby, const SiteRole& role) {
   if (role.progress.complete_ms == 0) return 0;
-  const std::int64_t skew = cluster.host(other(standby).nodes.front()).wall_skew_ms();
-  return role.progress.complete_ms - wall_origin_ - static_cast<Ms>(skew);
+  const auto shown = static_cast<std::int64_t>(role.progress.complete_ms - wall_origin_);
+  return static_cast<Ms>(std::max<std::int64_t>(shown - other(standby).highest_skew_ms, 1));
 }
 
 bool Sites::operate(const Site& site, const Action& action) {

@@ -44,6 +44,8 @@ struct Site {
   bool has_clients = false;  // applications may use it
   int faults = 0;            // under way
   Ms last_fault = 0;         // when one ended
+  // The most that the wall clock of any of its nodes has been ahead.
+  std::int64_t highest_skew_ms = 0;
 };
 
 // The queue, its epoch, the master's node and the number of that node's starts.
@@ -92,7 +94,8 @@ class Sites {
   bool is_in_state(const Site& site, SiteState state);
   std::optional<MasterId> master(const Site& site, const std::string& queue);
   std::optional<queue::QueueStats> stats(const Site& site, const std::string& queue);
-  // Converts the standby's `complete_ms` to the time of the simulation. 0 stays 0.
+  // Converts the standby's `complete_ms` to the earliest simulated time that it can mean. 0 stays
+  // 0.
   Ms complete_time(const Site& standby, const SiteRole& role);
   // Returns true if the change is known to have been made.
   bool operate(const Site& site, const Action& action);
@@ -105,6 +108,7 @@ class Sites {
   Management management{cluster, fibers};
   // Of each node, in bytes. 0: the default.
   std::uint64_t feed_budget = 0;
+  Ms clock_steps = 0;  // their sum, at both sites
   bool has_faults = false;
   bool has_traffic = false;
   bool may_halt = false;

@@ -58,7 +58,8 @@ TEST_CASE("a standby keeps its promises") {
                       "tokens cut by a forced promotion", "token found", "planned switch",
                       "client sent to a site that must refuse it", "feed overflowed", "requeued",
                       "purged", "queue deleted", "known key sent again", "copy converged",
-                      "offset checked at the other site", "stored offset checked"});
+                      "offset checked at the other site", "stored offset checked",
+                      "refused by a length limit", "fault: full disk", "fault: clock step"});
   if (count < 500) return;
   expect_all(counts,
              {"switch interrupted while draining", "switch interrupted while demoted",

@@ -51,7 +51,8 @@ void Story::set_up() {
       {"plain", QueueKind::kPlain},         {"priorities", QueueKind::kPriorities},
       {"purged", QueueKind::kPurged},       {"redeclared", QueueKind::kRedeclared},
       {"unique", QueueKind::kDeduplicated}, {"delayed", QueueKind::kDelayed},
-      {"retried", QueueKind::kRetried}};
+      {"retried", QueueKind::kRetried},     {"grouped", QueueKind::kGrouped},
+      {"limited", QueueKind::kLimited}};
   applications_.push_back(make_queue_application(s_, kArchiveQueue, QueueKind::kUnconsumed));
   for (const auto& [name, kind] : kQueues) {
     if (s_.chance(0.3)) applications_.push_back(make_queue_application(s_, name, kind));
