@@ -91,6 +91,11 @@ void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& deli
         std::ranges::any_of(queue_.former_replicas_returned, failed_the_page)) {
       return s_.ledger.note("restored again to a former replica");
     }
+    // So is a message that another queue sends again for lack of that confirm.
+    if (!message.goes_straight_to(queue_) && !queue_.former_replicas_returned.empty() &&
+        queue_.former_replicas_returned.back() >= since) {
+      return s_.ledger.note("passed on again to a former replica");
+    }
     // A repeated page is new to a queue that was deleted and declared again.
     const std::vector<Deletion>& deletions = message.first_queue->deletions;
     if (message.is_restored && !deletions.empty() && deletions.back().time >= message.sent) return;
