@@ -1,5 +1,6 @@
 #include "queue/registry/unused_directories.h"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <unordered_set>
@@ -22,7 +23,9 @@ Leftover classify_leftover(runtime::Disk& disk, const std::string& directory, ru
   const auto names = disk.list(directory);
   if (!names.ok()) return Leftover::kForeign;
   if (names.value().empty()) return Leftover::kObsolete;
-  const auto content = disk.content(directory + "/queue");
+  // The identity gets its name at the first sync, which may come after many segments.
+  const bool is_named = std::ranges::count(names.value(), "queue") != 0;
+  const auto content = disk.content(directory + (is_named ? "/queue" : "/queue.new"));
   if (!content.ok()) return Leftover::kForeign;
   const auto identity = store::read_identity(runtime::as_bytes(content.value()), directory);
   if (identity.status().code() == runtime::Code::kUnsupported) return Leftover::kForeign;

@@ -70,6 +70,10 @@ TEST_CASE_IN(kTop, "shared bodies: a node that returns frees the replicas it los
     REQUIRE_FALSE(body_files(drive, directory(queue)).empty());
     world.propose(cluster::metadata::DeleteQueue{"/", queue, world.record(queue)->qid});
   }
+  // As if the node had stopped before this replica's first sync.
+  const std::string unfinished = directory(kSharing.front());
+  drive.damage(unfinished + "/queue.new", drive.content(unfinished + "/queue").value());
+  for (const char* name : {"/queue", "/index"}) drive.damage(unfinished + name, std::nullopt);
   world.brokers.start_all();
   CHECK(world.await([&] {
     return std::ranges::none_of(drive.paths(), [&](const std::string& path) {
