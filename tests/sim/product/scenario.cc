@@ -37,7 +37,7 @@ Scenario::Scenario(std::uint64_t seed, const Extras& extras)
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
-  cluster.sizes.write_window_bytes = 1;           // queues take turns
+  cluster.sizes.write_window_bytes = 1;  // queues take turns
   // Queues page their messages out. A watermark of 0 leaves them no memory at all.
   if (chance(0.2)) cluster.memory_budget = seed % 2 == 0 ? 0 : 4096;
   if (has_streams) {
