@@ -8,6 +8,7 @@
 #include "broker/runtime/stray_letter.h"
 #include "broker/runtime/text/parse_number.h"
 #include "cluster/metadata/views/queue_view.h"
+#include "queue/registry/held_directories.h"
 #include "queue/registry/missed_deletions.h"
 #include "queue/registry/unused_directories.h"
 #include "queue/store/deleted/deletion_writer.h"
@@ -170,6 +171,10 @@ void Recovery::start(std::function<void(const Status&)> done) {
   missed_ = std::make_unique<MissedDeletions>(stores_, std::exchange(deletions_, {}));
   remove_unused_directories(stores_, view_, [node = shard_.node()](const QueueRecord& record) {
     return shard_of(record, node) || is_unled(record, node);
+  });
+  held_ = std::make_unique<HeldDirectories>(stores_, view_);
+  view_.for_each_queue([this](const std::shared_ptr<const QueueRecord>& record) {
+    if (is_unled(*record, shard_.node())) held_->hold(*record);
   });
   for (std::size_t each = 0; each < shards_; ++each) {
     auto letter = std::make_unique<Begin>();
@@ -485,6 +490,7 @@ void Recovery::ready(const Ready& letter) {
   if (failure_.ok()) failure_ = letter.status;
   if (++ready_ < shards_) return;
   if (!failure_.ok()) return std::exchange(done_, nullptr)(failure_);
+  held_->watch();
   for (std::size_t each = 0; each < shards_; ++each) {
     shard_.post(self_, at(each), std::make_unique<Serve>());
   }

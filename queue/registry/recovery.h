@@ -24,6 +24,7 @@
 
 namespace ringtail::queue {
 
+class HeldDirectories;
 class MissedDeletions;
 
 // One per shard, on its thread; all of them before start() is called on shard 0.
@@ -104,6 +105,7 @@ class Recovery final : public runtime::Actor, private store::JournalUser {
 
   Deletions deletions_;
   std::unique_ptr<MissedDeletions> missed_;  // on shard 0
+  std::unique_ptr<HeldDirectories> held_;    // on shard 0
   std::set<Qid> missed_queues_;
 
   std::unique_ptr<store::JournalReader> reader_;

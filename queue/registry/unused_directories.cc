@@ -1,6 +1,5 @@
 #include "queue/registry/unused_directories.h"
 
-#include <algorithm>
 #include <memory>
 #include <string>
 #include <unordered_set>
@@ -23,9 +22,7 @@ Leftover classify_leftover(runtime::Disk& disk, const std::string& directory, ru
   const auto names = disk.list(directory);
   if (!names.ok()) return Leftover::kForeign;
   if (names.value().empty()) return Leftover::kObsolete;
-  // The identity gets its name at the first sync, which may come after many segments.
-  const bool is_named = std::ranges::count(names.value(), "queue") != 0;
-  const auto content = disk.content(directory + (is_named ? "/queue" : "/queue.new"));
+  const auto content = disk.content(store::identity_file(directory, names.value()));
   if (!content.ok()) return Leftover::kForeign;
   const auto identity = store::read_identity(runtime::as_bytes(content.value()), directory);
   if (identity.status().code() == runtime::Code::kUnsupported) return Leftover::kForeign;

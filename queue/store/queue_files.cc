@@ -29,13 +29,8 @@ constexpr std::size_t kWriteBackBytes = 16 * 1024;
 // A start keeps such a directory if its queue has no master. An index of the same replica must
 // stay: an empty queue gives up its store, and the journal's checkpoint still relies on that index.
 bool has_earlier_replica(Disk& disk, const std::string& directory, runtime::Qid stored) {
-  if (!disk.open(directory + "/index", OpenMode::kRead).ok()) return false;
-  const auto content = disk.content(directory + "/queue");
-  if (!content.ok()) return false;
-  const auto found = read_identity(runtime::as_bytes(content.value()), directory);
-  if (!found.ok()) return false;
-  const runtime::Qid other = found.value().qid;
-  return queue_of(other) != queue_of(stored) || copy_of(other) < copy_of(stored);
+  const auto other = replica_in(disk, directory);
+  return other && (queue_of(*other) != queue_of(stored) || copy_of(*other) < copy_of(stored));
 }
 
 }  // namespace
@@ -46,6 +41,21 @@ runtime::DiskLane directory_lane(const std::string& directory) {
 }
 
 std::string segment_file_name(std::uint64_t number) { return fmt::format("{:010}.seg", number); }
+
+std::string identity_file(const std::string& directory, const std::vector<std::string>& names) {
+  return directory + (std::ranges::count(names, "queue") != 0 ? "/queue" : "/queue.new");
+}
+
+std::optional<runtime::Qid> replica_in(Disk& disk, const std::string& directory) {
+  const auto names = disk.list(directory);
+  const auto is_identity = [](const std::string& name) { return name.starts_with("queue"); };
+  if (!names.ok() || std::ranges::all_of(names.value(), is_identity)) return std::nullopt;
+  const auto content = disk.content(identity_file(directory, names.value()));
+  if (!content.ok()) return std::nullopt;
+  const auto found = read_identity(runtime::as_bytes(content.value()), directory);
+  if (!found.ok()) return std::nullopt;
+  return found.value().qid;
+}
 
 void set_unknown_directory_aside(Disk& disk, const std::string& directory,
                                  const std::string& set_aside, std::uint64_t suffix,

@@ -24,6 +24,11 @@ namespace ringtail::queue::store {
 runtime::DiskLane directory_lane(const std::string& directory);
 
 std::string segment_file_name(std::uint64_t number);
+// The path of the identity among a directory's files. It gets its final name at the first sync,
+// which may come after many segments.
+std::string identity_file(const std::string& directory, const std::vector<std::string>& names);
+// The qid that a directory's files have, if it holds more than a readable identity. Blocks.
+std::optional<runtime::Qid> replica_in(runtime::Disk& disk, const std::string& directory);
 // Moves it into `set_aside`, under its name and `suffix`, and logs the reason. Blocks.
 void set_unknown_directory_aside(runtime::Disk& disk, const std::string& directory,
                                  const std::string& set_aside, std::uint64_t suffix,

@@ -212,9 +212,10 @@ class StoreShard {
   std::string set_directory_aside(const std::string& directory);
   // The same for those that a former start of the node had no time for.
   runtime::Status remove_gone();
+  // An unused name for a directory that is being removed. A start removes what has such a name.
+  std::string name_of_gone(const std::string& directory);
 
  private:
-  std::string name_of_gone(const std::string& directory);
   void add_trash(std::string directory);
   void remove_some();
 
